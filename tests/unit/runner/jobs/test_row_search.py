@@ -8,12 +8,16 @@ import unicodedata
 import zipfile
 
 import numpy as np
+import pandas as pd
 import pytest
 
 from harness.samples.staff import staff
+from polyshare.core.domain.job_request import CONTRACT_REVISION
 from polyshare.core.domain.metadata import check_fields
 from polyshare.core.domain.row_values import FIELD, Reveal, RowValueFinding, as_field, from_field, shown_by_paths
 from polyshare.runner.jobs.row_search import find_row_values
+from polyshare.runner.jobs.steps import perform
+from polyshare.runner.sandbox import environment
 
 TABLE = staff().to_csv(index=False).encode()
 NAMES = json.dumps(staff().name.tolist()).encode()
@@ -30,6 +34,39 @@ def search(tmp_path):
         return list(map(str, findings))
 
     return found
+
+
+@pytest.mark.parametrize(
+    ("table", "has_rows"),
+    [
+        (staff().head(3), True),
+        (staff().head(3)[["name", "team"]].set_axis(["a", "b"], axis=1), True),
+        (staff(), False),  # the registry finds exact copies, before the training
+        (pd.DataFrame({"rate": np.linspace(0.013, 0.9, 30), "momentum": np.linspace(0.51, 0.97, 30)}), False),
+        (pd.DataFrame({"team": staff().team.unique(), "weight": 0.37}), False),
+    ],
+    ids=["excerpt", "renamed", "copy", "settings", "categories"],
+)
+def test_a_table_in_the_source_counts_if_it_has_rows_of_the_data(tmp_path, table, has_rows):
+    for folder in ("model", "data/train", "code"):
+        (tmp_path / folder).mkdir(parents=True)
+    (tmp_path / "data/train/staff.csv").write_bytes(TABLE)
+    table.to_csv(tmp_path / "code/sample.csv", index=False)
+    source = {"sample.csv": tmp_path / "code/sample.csv"}
+    findings = find_row_values(tmp_path / "model", tmp_path / "data", None, source=source)
+    assert list(map(str, findings)) == ["rows: a table in the source's sample.csv"] * has_rows
+
+
+@pytest.mark.slow
+@pytest.mark.exhaustive
+def test_a_training_searches_its_source_but_not_its_work_files(platform, client, place):
+    excerpt = staff().head(3).to_csv(index=False).encode()
+    program = b"import shutil\nshutil.copy('sample.csv', 'work.csv')\nopen('trained.cbm', 'w').write('CBM1 trained')"
+    channels = {"train": {"staff.csv": TABLE}, "code": {"train.py": program, "sample.csv": excerpt}}
+    image = environment.resolve_environment("uv:sklearn")
+    job = platform.add("train", channels, environment=image, contract=CONTRACT_REVISION, observe=False)
+    perform(job, client, place)
+    assert platform.completions[job.id]["metadata"][FIELD] == "rows: a table in the source's sample.csv"
 
 
 def encoding(*categories):

@@ -22,16 +22,22 @@ _NOT_SEARCHED = RowValueFinding(Reveal.ROWS, "any values in the model's files, w
 
 
 def find_row_values(
-    model: Path, channels: Path, metrics: Path | None, parameters: Mapping[str, str] | None = None
+    model: Path,
+    channels: Path,
+    metrics: Path | None,
+    parameters: Mapping[str, str] | None = None,
+    source: Mapping[str, Path] | None = None,
 ) -> list[RowValueFinding]:
     """Returns the findings about values of the data's rows in the folder `model`. A failed search is a finding too.
 
     `channels` has a folder for each input. The data are parsed with the training's `parameters`. The names in the file
-    `metrics` are searched too, because the model's readers see them.
+    `metrics` are searched too, because the model's readers see them. So are the tables of the training's source code,
+    which `source` has by their paths.
     """
     environ = {name: value for name, value in os.environ.items() if name.startswith(("PYTHON", "LD_"))} | _SMALL_ARROW
     command = [sys.executable, "-P", "-m", __name__, str(model), str(channels), str(metrics or "")]
-    stated = json.dumps(dict(parameters or {})).encode()
+    tables = {path: str(file) for path, file in (source or {}).items()}
+    stated = json.dumps({"parameters": dict(parameters or {}), "source": tables}).encode()
     try:
         done = subprocess.run(command, input=stated, env=environ, capture_output=True, timeout=_TIMEOUT, check=True)
     except (subprocess.SubprocessError, OSError):

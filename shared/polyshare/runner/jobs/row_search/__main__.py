@@ -1,8 +1,8 @@
 """The child process that searches a model's files for values of its training rows, and prints the findings.
 
 Its command is `python -m polyshare.runner.jobs.row_search MODEL CHANNELS METRICS`, and its standard input has the
-training's parameters as JSON. It limits its own CPU time and memory. A *suspect* is a group of values in the model that
-may come from rows.
+training's `parameters` and the tables of its `source`, as JSON. It limits its own CPU time and memory. A *suspect* is a
+group of values in the model that may come from rows.
 """
 
 from __future__ import annotations
@@ -12,6 +12,7 @@ import resource
 import sys
 from collections import defaultdict
 from collections.abc import Mapping
+from dataclasses import replace
 from pathlib import Path
 
 from polyshare.core.domain.row_values import Reveal, RowValueFinding, as_field, in_files
@@ -25,10 +26,15 @@ _TABLE = "a table"
 _UNCOMPARED = "values that polyshare could not compare with all the data"
 
 
-def search(model: Path, channels: Path, metrics: Path | None, parameters: Mapping[str, str]) -> list[RowValueFinding]:
+def search(
+    model: Path, channels: Path, metrics: Path | None, parameters: Mapping[str, str], source: Mapping[Path, str]
+) -> list[RowValueFinding]:
     data = Data(channels, parameters)
     files = {file: file.relative_to(model).as_posix() for file in sorted(model.rglob("*")) if content.is_file(file)}
     suspects, tables = _candidates(files, parameters.get("charset"))
+    source_suspects, source_tables = _candidates_in_source(source, data, parameters.get("charset"))
+    suspects += source_suspects
+    tables += source_tables
     if metrics:
         suspects += [("the names of its metrics", suspect) for suspect in suspects_in_metrics(metrics)]
     values = {value for _, suspect in suspects for value in suspect.values}
@@ -60,6 +66,19 @@ def _candidates(
             else:
                 suspects.append((path, found))
     return suspects, tables
+
+
+def _candidates_in_source(
+    source: Mapping[Path, str], data: Data, charset: str | None
+) -> tuple[list[tuple[str, SuspectValues]], list[tuple[str, TableHead]]]:
+    """As `_candidates`, for the source's tables. The registry finds the exact copies of an input's files.
+
+    The source precedes the training, so a table's length alone is no sign of predictions for the data's rows.
+    """
+    copies = set(data.copies_among(source)) if source else set()
+    files = {file: f"the source's {path}" for file, path in source.items() if file not in copies}
+    suspects, tables = _candidates(files, charset)
+    return suspects, [(path, replace(table, named_as_table=False)) for path, table in tables]
 
 
 def _reveals(suspect: SuspectValues, data: Data) -> bool:
@@ -100,5 +119,7 @@ if __name__ == "__main__":
         resource.setrlimit(limited, (limit if hard == resource.RLIM_INFINITY else min(limit, hard), hard))
     sys.meta_path.insert(0, _WithoutPandas())
     model, channels, metrics = sys.argv[1:]
-    findings = search(Path(model), Path(channels), Path(metrics) if metrics else None, json.load(sys.stdin))
+    stated = json.load(sys.stdin)
+    source = {Path(file): path for path, file in stated["source"].items()}
+    findings = search(Path(model), Path(channels), Path(metrics) if metrics else None, stated["parameters"], source)
     sys.stdout.buffer.write(as_field(findings).encode(errors="replace"))

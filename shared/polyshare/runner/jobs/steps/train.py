@@ -12,7 +12,7 @@ from msgspec.structs import asdict
 
 from polyshare.core.api import CompleteJob, JobDocument
 from polyshare.core.domain import row_values
-from polyshare.core.domain.channels import PACKAGES
+from polyshare.core.domain.channels import CODE, PACKAGES
 from polyshare.core.domain.manifest import Entry
 from polyshare.core.domain.saved import INTERRUPTED, LOST_ATTEMPT, RESUMED, RESUMED_WORK
 from polyshare.core.domain.selection import few
@@ -201,9 +201,17 @@ def _row_values(attempt: Attempt, entries: list[Entry], *, is_trainer: bool) -> 
     findings = row_values.shown_by_paths((entry.path for entry in entries), attempt.record.unrecognised)
     layout = attempt.layout
     metrics = None if is_trainer else layout.output / results.METRICS  # a built-in trainer's have fixed names
-    findings += find_row_values(layout.model, layout.data, metrics, _reading(attempt))
+    findings += find_row_values(layout.model, layout.data, metrics, _reading(attempt), _source_tables(attempt))
     attempt.record.is_searched_for_row_values = True
     return {row_values.FIELD: row_values.as_field(findings)} if findings else {}
+
+
+def _source_tables(attempt: Attempt) -> dict[str, Path]:
+    """The tables of the training's source, by their paths, unless the program has removed them or made them links."""
+    code = attempt.layout.code.resolve()
+    paths = (entry.path for entry in inputs.entries_of(attempt.document, CODE))
+    tables = {path: code / path for path in paths if row_values.is_named_as_table(path)}
+    return {path: file for path, file in tables.items() if file.is_file() and file.resolve() == file}
 
 
 def _reading(attempt: Attempt) -> dict[str, str]:
