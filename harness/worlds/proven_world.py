@@ -75,10 +75,10 @@ class ProvenWorld:
         folder.mkdir(exist_ok=True)
         (folder / "polyshare.json").write_bytes(msgspec.json.encode(document))
 
-    def verify(self, path: Path, *, pinned: Any = None, node: bool = True) -> Report:
+    def verify(self, path: Path, *, pinned: Any = None, node: bool = True, **options: Any) -> Report:
         root = pinned or self.ledger.trust_root()
         root = replace(root, finality=root.finality or self.ledger.finality())
-        return verify(path, root, source=ProofSource(lambda document: self.ask(document)) if node else None)
+        return verify(path, root, source=ProofSource(lambda document: self.ask(document)) if node else None, **options)
 
     def ask(self, document: AssetDocument) -> LedgerProof:
         return self.ledger.prove(bytes.fromhex(document.address[2:]))

@@ -38,7 +38,8 @@ def test_chosen_files_are_fetched_and_proven(stack: Machine, dataset: str, tmp_p
     stack.polyshare("fetch", dataset, "train", "*.bin", "-o", str(tmp_path))
     there = sorted(str(path.relative_to(tmp_path)) for path in tmp_path.rglob("*") if path.is_file())
     assert there == ["large.bin", "polyshare.json", "train/a.csv", "train/b.csv"]
-    report = stack.polyshare("verify", str(tmp_path)).stdout
+    assert "--partial" in stack.polyshare("verify", str(tmp_path), expect=2).stdout
+    report = stack.polyshare("verify", str(tmp_path), "--partial").stdout
     assert "3 files" in report
     assert "1 others of the asset were not checked" in report
     assert "no file matches 'nothing'" in stack.polyshare("fetch", dataset, "nothing", "-o", "x", expect=1).stderr

@@ -172,7 +172,7 @@ Storage.download(sys.argv[1], sys.argv[2])
     folder = tmp_path / "models" / "export-model"
     found = {path.relative_to(folder).as_posix() for path in folder.glob("**/*.*")}
     assert found == {"labels.txt", "1/model.onnx", "1/certificate.json", "1/polyshare.json"}
-    assert stack.client().verify(folder / "1").verdict == "verified"
+    assert stack.client().verify(folder / "1", partial=True).verdict == "verified"
     run(tools, program, served["storageUri"], tmp_path / "none", expect=1)
     stack.polyshare("revoke", served["storageUri"].split("/")[-3], "--reason", "wrong labels")
     run(tools, program, served["storageUri"], tmp_path / "none", expect=1, **{"127.0.0.1-headers": headers})

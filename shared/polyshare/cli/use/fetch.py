@@ -107,7 +107,8 @@ def fetch(
         if fetched.revoked_sources:
             echo(style(f"warning: REVOKED sources: {', '.join(fetched.revoked_sources)}", fg="yellow"), err=True)
         if part == "main":  # `polyshare verify` checks only the main files
-            following(f"polyshare verify {shell.quote(folder)}")
+            option = " --partial" if paths else ""
+            following(f"polyshare verify {shell.quote(folder)}{option}")
 
     out.answer(answer, print_text)
 

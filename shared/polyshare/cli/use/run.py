@@ -201,7 +201,9 @@ def _onnx(out: Output, model: str, trust: Path | None, allow_revoked: bool, no_s
         only = for_predictor(document)
         fetched = client.fetch(document, Path(folder), paths=only, progress=out.progress, allow_revoked=allow_revoked)
         if no_sandbox:
-            _require_verified_translation(client.verify(folder), model, _ONLY_TRANSLATIONS.format(no_sandbox))
+            _require_verified_translation(
+                client.verify(folder, partial=True), model, _ONLY_TRANSLATIONS.format(no_sandbox)
+            )
         _warn_of_sources(out, model, fetched.revoked_sources)
         yield Path(folder) / _onnx_files(document)[0]
 

@@ -194,7 +194,9 @@ class CopiedRegistry:
             self.connection, document, folder, only, part="main", force=True, progress=self.progress, allow_revoked=True
         )
         root, source = self.trust_root(), proof_source(self.connection)
-        report = verify(folder, root, source=source, progress=self.progress, allow_revoked=self.policy.allow_revoked)
+        report = verify(
+            folder, root, source=source, progress=self.progress, reduced=True, allow_revoked=self.policy.allow_revoked
+        )
         return _copy(folder, report, self.policy)
 
     def translation(self, document: AssetDocument) -> AssetDocument:
@@ -226,7 +228,7 @@ def verified(folder: Path, trust_root: TrustRoot, policy: Policy) -> Copy:
 
     The copy of a delivery is its translation.
     """
-    report = verify(folder, with_accepted_log(trust_root), allow_revoked=policy.allow_revoked)
+    report = verify(folder, with_accepted_log(trust_root), reduced=True, allow_revoked=policy.allow_revoked)
     if not is_delivery(folder):
         return _copy(folder, report, policy)
     from polyshare.verify.checks import DeliveryReport

@@ -38,7 +38,7 @@ from polyshare.toolkit import pickled
 from polyshare.verify.checks.delivery_files import is_delivery
 from polyshare.verify.checks.freshness import with_freshness
 from polyshare.verify.checks.local_files import LocalFiles as LocalFiles
-from polyshare.verify.checks.local_files import identify
+from polyshare.verify.checks.local_files import identify, requiring_all_files
 from polyshare.verify.checks.lookup import DocumentSource, ProfileLike
 from polyshare.verify.checks.proof import ProofSource as ProofSource
 from polyshare.verify.checks.proof import ProvenState, Rewritten, Vouched, check_block
@@ -98,6 +98,7 @@ def verify(
     profile: ProfileLike | None = None,
     rpc: str | None = None,
     partial: bool = False,
+    reduced: bool = False,
     allow_revoked: bool = False,
     max_age: float | None = None,
 ) -> Report:
@@ -114,7 +115,8 @@ def verify(
         progress: Receives the progress of hashing.
         profile: Supplies the defaults of `trust_root` and `rpc`.
         rpc: The URL of a ledger node, used if there is no `source`.
-        partial: Accept missing files.
+        partial: Accept missing files, even if the document doesn't list them.
+        reduced: Accept a folder whose document lists only some of the asset's files, if those are all there.
         allow_revoked: Accept revoked sources, but no revoked asset.
         max_age: The verdict is undecided if the proof is older than this many seconds.
     """
@@ -137,6 +139,8 @@ def verify(
         return with_freshness(report, max_age)
 
     found = identify(path, client, progress, proof, partial=partial)
+    if path.is_dir() and not (partial or reduced):
+        found = requiring_all_files(found)
     return _worst([check(files) for files in (found, *found.others)])
 
 

@@ -35,6 +35,7 @@ from polyshare.verify.document import (
 from polyshare.verify.earlier.format_1 import current_document, read_former
 
 _MAX_ASSETS = 50  # with the same content: one page of a search
+_REDUCED = "the proof lists only some of the asset's files: get the others too, or accept missing files with --partial"
 
 
 @dataclass(frozen=True, slots=True)
@@ -77,6 +78,15 @@ def identify(
     if place := _place(path):
         return _documented(*place, client, progress, partial)
     return _unnamed(path, client, progress)
+
+
+def requiring_all_files(found: LocalFiles) -> LocalFiles:
+    """Leave the check of a folder's files open if its document omits files. Any sender can reduce a document."""
+    content = content_of(found.document) if found.document else None
+    is_reduced = content is not None and content.total is not None
+    if not (found.partial and is_reduced):
+        return found
+    return replace(found, checks=[Check(CheckName.FILES, Outcome.OPEN, _REDUCED)])
 
 
 def is_asset_file(path: Path) -> bool:

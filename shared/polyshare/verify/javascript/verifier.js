@@ -447,6 +447,9 @@ function checkFiles(document, files, partial) {
   demand(partial || !missing.length, `missing, or not a regular file: ${missing.slice(0, 5).join(', ')}${more}`)
   if (!present) throw new Refuted("none of the asset's files are here")
   const total = totalOf(document)
+  if (!partial && total !== present) {
+    throw new Open("the proof lists only some of the asset's files: get the others too, or accept missing files with --partial")
+  }
   const absent = total === null ? 'any' : total - present
   return `${present} file${present === 1 ? '' : 's'}, as registered${absent ? `; ${absent} others of the asset were not checked` : ''}`
 }

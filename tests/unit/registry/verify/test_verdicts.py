@@ -62,12 +62,15 @@ def test_listed_files_must_be_there(world: ProvenWorld) -> None:
 
 
 def test_total_of_a_partial_proof_is_the_sealed_one(world: ProvenWorld) -> None:
-    def part(total: int, **sealed: int) -> dict[str, str]:
+    def part(total: int, *, partial: bool = True, **sealed: int) -> dict[str, str]:
         whole = world.add(Kind.DATASET, "four", dict.fromkeys("abcd", b"1"), None, **sealed)
         document: Any = only(whole, FileList.of(manifest_of(files_of(whole))), "a".__eq__)
         document.content.total = total
-        return shown(world, document, *"bcd")
+        return shown(world, document, *"bcd", partial=partial)
 
+    unasked = part(4, files=4, partial=False)
+    assert unasked["verdict"] == "2 NOT VERIFIED: a claim could not be checked"
+    assert "lists only some of the asset's files" in unasked["identity"]
     assert part(4, files=4)["verdict"] == PARTIAL
     assert part(3, files=4)["verdict"] == REFUTED
     assert part(3)["identity"].endswith("; any others of the asset were not checked")

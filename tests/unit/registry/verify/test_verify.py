@@ -69,8 +69,9 @@ def test_document_can_prove_a_file_without_listing_the_others(world: Any) -> Non
     folder = world.fetch(part)
     for path in world.files[part.id].keys() - {"train/a.csv"}:
         (folder / path).unlink()
-    report = world.verify(folder)
-    assert report.verdict == "verified", report.checks
+    assert world.verify(folder).verdict == world.verify(folder / "train").verdict == "undecided"
+    assert world.verify(folder, partial=True).verdict == world.verify(folder, reduced=True).verdict == "verified"
+    assert world.verify(folder / "train" / "a.csv").verdict == "verified"
     (folder / "train" / "a.csv").write_text("forged")
     assert world.verify(folder).exit_code == 1
     listed = msgspec.structs.replace(part.content.files[0], digest=str(digest_bytes(b"forged")), size=6)
