@@ -1,6 +1,7 @@
-"""The tests of one part import no part above it, not even through the harness."""
+"""The tests of a part import no part above it, not even through the harness. Few modules know earlier releases."""
 
 import ast
+import re
 from functools import cache
 
 import pytest
@@ -48,3 +49,19 @@ def test_the_tests_of_a_part_import_no_higher_part(part):
     files = with_helpers((ROOT / "tests/unit" / part).rglob("*.py"))
     assert files
     assert {file for file in files for name in imported_by(file) if f"{name}.".startswith(higher)} == set()
+
+
+def test_only_the_code_for_earlier_data_names_a_release():
+    release = re.compile(r"(?<!SQLite )\b(releases? 0\.\d|formats? \d+\b)", re.IGNORECASE)
+    library = ROOT / "shared/polyshare"
+    others = (file for file in library.rglob("*.py") if not {"earlier", "format_1", "migrations"} & {*file.parts})
+    naming = {str(file.relative_to(library)) for file in others if release.search(file.read_text())}
+    assert naming == {  # these refuse or convert a whole registry
+        "cli/operate/check.py",
+        "cli/operate/upgrade.py",
+        "cli/table.py",
+        "registry/catalogue/migrate.py",
+        "stack/folder/formats.py",
+        "stack/folder/migration.py",
+        "stack/upgrade.py",
+    }
