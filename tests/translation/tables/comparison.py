@@ -18,7 +18,7 @@ _THREADS = 1  # for both files, because threads change the order of a forest's s
 def difference(made: Translated, fresh: Path, native: Path, *, has_names: bool = True) -> str:
     """Describe how the answers differ; empty if they agree. The file `native` has `numbers`, `label` or both."""
     document = certificate.decode_certificate(made.certificate.read_bytes())
-    parameters = {} if has_names else {"by_position": "true"}
+    parameters = {"empty_rows": "true"} if has_names else {"empty_rows": "true", "by_position": "true"}
     try:
         outputs = dict(Predictor(made.model, document.rules(), threads=_THREADS).predict(fresh, parameters).outputs)
     except (Refused, Unreadable) as error:
@@ -51,7 +51,11 @@ def of_standalone(made: Translated, fresh: Path, outputs: dict[str, np.ndarray])
         return f"standalone.onnx: {made.metadata['standalone']}"
     device.check_in_oldest_runtime(file.parent)
     columns = device.columns_of(fresh.read_text("utf-8"))
-    return device.difference(device.run(file, columns, _THREADS), outputs)
+    found = device.run(file, columns, _THREADS)
+    compared = ~(device.empty_rows(file, columns) & found["refused"].ravel().astype(bool))  # no parameter reaches it
+    if compared.all():
+        return device.difference(found, outputs)
+    return device.difference(*({name: rows[compared] for name, rows in one.items()} for one in (found, outputs)))
 
 
 def _allowed(numbers: np.ndarray, output: agreement.Output) -> np.ndarray:

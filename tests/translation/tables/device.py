@@ -48,6 +48,12 @@ def run(file, columns, threads=0):
     return {output.name: array for output, array in zip(session.get_outputs(), session.run(None, feed), strict=True)}
 
 
+def empty_rows(file, columns):
+    """For each row, whether it has no value in any column that the file takes."""
+    described = json.loads(file.with_suffix(".json").read_bytes())
+    return np.all([[cell in _GAPS for cell in columns[one["name"]]] for one in described["inputs"]], axis=0)
+
+
 def answer_picture(session, file):
     """The outputs for an image file, which the device decodes as the file's description says."""
     (described,) = json.loads(session.get_modelmeta().custom_metadata_map["polyshare"])["inputs"]
