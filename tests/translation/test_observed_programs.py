@@ -239,6 +239,7 @@ def test_examples_refuse_a_missing_step_and_confirm_its_description(trainings, t
     assert failure.value.details[0].startswith("polyshare-examples.csv, line 2: expected")
     predictor, made = trainings.translate(trained, signature={"answer_scale": {"mean": [0], "std": [100]}})
     assert made.metadata["answers"] == "checked on 30 examples (prediction)"
+    assert made.metadata["checked_examples"] == 30
     assert predictor.predict([{"a": 2, "c": 3}]).notices == []
 
 

@@ -1,7 +1,7 @@
 """Names of files and metadata fields of a translation, which is a model converted to ONNX.
 
-The standalone files are for devices. The fields mark a translation whose answers differ from the examples of the
-training program's answers.
+The standalone files are for devices. The fields say whether a translation agrees with the examples of the training
+program's answers.
 """
 
 from __future__ import annotations
@@ -13,6 +13,7 @@ from polyshare.core.domain.saved import OBSERVED
 
 STANDALONE = ("standalone.onnx", "standalone.json")  # the model that takes raw columns; its description and test
 OTHER_ANSWERS = "other_answers"  # a field of a checkpoint's or a smaller model's translation, if its examples differ
+CHECKED_EXAMPLES = "checked_examples"  # a field of a translation that agrees with examples: their number
 REFUTES = "refutes"  # a field of a translation that failed its examples: the digest of its ONNX file
 REFUTED = "the examples of its owner refute it"  # the reason of a revocation
 

@@ -1,9 +1,8 @@
-"""Derives the field `scored_on` from the report of an old training.
-
-Up to release 0.9.0, only a sentence of the report said on which rows the scores were measured.
-"""
+"""Derives today's fields from the sentences that a training or a translation stored up to release 0.9.0."""
 
 from __future__ import annotations
+
+from collections.abc import Mapping
 
 from polyshare.toolkit.reports import StoredReport, Topic
 
@@ -19,3 +18,8 @@ def scored_on(report: StoredReport) -> str:
             count = text.split()[-2]
             found.append(f"test: the {count} rows of the test files")
     return "; ".join(found)
+
+
+def says_checked(result: Mapping[str, object]) -> bool:
+    """Whether a translation's result without the field `checked_examples` agreed with examples."""
+    return str(result.get("answers")).startswith("checked on")

@@ -21,7 +21,7 @@ from typing import TypeVar
 import msgspec
 
 from polyshare.core.disk.hashing import hash_file
-from polyshare.core.domain.translations import OTHER_ANSWERS
+from polyshare.core.domain.translations import CHECKED_EXAMPLES, OTHER_ANSWERS
 from polyshare.errors import Invalid
 from polyshare.runner.sandbox.limits import Limits
 from polyshare.runner.sandbox.run import Prepared
@@ -142,6 +142,8 @@ def _translate(runs: Runs, options: ConversionOptions, work_files: Path | None) 
     metadata = certify.metadata_of(document, evidence.notes())
     if evidence.checked and evidence.checked.problem:
         metadata[OTHER_ANSWERS] = evidence.checked.problem
+    elif evidence.checked:
+        metadata[CHECKED_EXAMPLES] = evidence.checked.examples
     return Translated(result / "model.onnx", path, metadata)
 
 

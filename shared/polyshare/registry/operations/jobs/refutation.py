@@ -13,7 +13,8 @@ import sqlalchemy as sa
 
 from polyshare.core.domain.assets import Caller, State
 from polyshare.core.domain.metadata import Metadata
-from polyshare.core.domain.translations import REFUTED, REFUTES
+from polyshare.core.domain.translations import CHECKED_EXAMPLES, REFUTED, REFUTES
+from polyshare.core.earlier.reports import says_checked
 from polyshare.registry.catalogue.assets import Asset, find_assets
 from polyshare.registry.catalogue.files import file_rows
 from polyshare.registry.catalogue.jobs import job_of
@@ -84,7 +85,7 @@ def _is_alike(connection: sa.Connection, ended: Asset, other: Asset, digest: obj
 
 
 def _is_checked(result: Mapping[str, Any]) -> bool:
-    return str(result.get("answers")).startswith("checked on")
+    return CHECKED_EXAMPLES in result or says_checked(result)
 
 
 def _result(translation: Asset) -> Mapping[str, Any]:

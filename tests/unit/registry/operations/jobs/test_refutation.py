@@ -15,7 +15,7 @@ from polyshare.registry.operations.reading.status import status
 from polyshare.registry.operations.recovery.suspect_answers import suspects
 from polyshare.runner.sandbox.sources import RELEASED
 
-CHECKED = {"answers": "checked on 9 examples (label)"}
+CHECKED = {"example": {"checked_examples": 9}, "stored example": {"answers": "checked on 9 examples (label)"}}
 THRESHOLD = "warning: the translation leaves out the threshold in a.json. If the answers depend on that, make it a part"
 
 
@@ -69,12 +69,13 @@ def test_owners_examples_revoke_a_translation_and_fail_its_repetition(world, mod
     assert "have refuted this translation" in translate(world, model, opset=15).reason
 
 
-@pytest.mark.parametrize("way_out", ["signature", "own_outputs", "example"])
+@pytest.mark.parametrize("way_out", ["signature", "own_outputs", *CHECKED])
 def test_each_way_out_gives_a_refuted_model_a_translation_again(world, model, way_out):
     translate(world, model)
     refute(world, model)
     options = {"signature": {"threshold": 0.2}, "own_outputs": True, "example": world.dataset({"b.csv": b"b\n1\n"}).id}
-    again = translate(world, model, metadata=CHECKED if way_out == "example" else {}, **{way_out: options[way_out]})
+    option = way_out.removeprefix("stored ")
+    again = translate(world, model, metadata=CHECKED.get(way_out, {}), **{option: options[option]})
     assert served(world, model) == again.id
     assert promote(world, model).moves
 
