@@ -11,6 +11,7 @@ import os
 import re
 import shutil
 import signal
+import sqlite3  # noqa: F401  # first: conda-forge's needs a newer libstdc++ than the one that some wheels would load
 import sys
 from collections.abc import Iterator
 from pathlib import Path
