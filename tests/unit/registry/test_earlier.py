@@ -6,7 +6,7 @@ import pytest
 from msgspec.structs import replace
 
 from harness.paths import VECTORS
-from polyshare.registry.earlier.certificates import ambiguous_units, labels_refused_rows
+from polyshare.registry.operations.earlier.answers import ambiguous_units, labels_refused_rows
 from polyshare.registry.operations.journal.changes import read_change
 from polyshare.runner.sandbox.sources import RELEASED
 from polyshare.runner.translation.certificate import Feature, Input, Standalone, decode_certificate

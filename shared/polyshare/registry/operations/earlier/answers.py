@@ -44,19 +44,19 @@ def known_faults(
 
 
 def _of_certificate(certificate: Certificate, translation: Asset) -> Iterator[AnswerProblem]:
-    if units := _ambiguous_units(certificate):
+    if units := ambiguous_units(certificate):
         yield AnswerProblem(f"it ignores the letter case of the units {few(units)}", "train it again")
-    if _labels_refused_rows(certificate, str((translation.request or {}).get("gate"))):
+    if labels_refused_rows(certificate, str((translation.request or {}).get("gate"))):
         yield AnswerProblem("its standalone file gives a refused row a real class", _TRANSLATE)
 
 
-def _ambiguous_units(certificate: Certificate) -> list[str]:
+def ambiguous_units(certificate: Certificate) -> list[str]:
     """The units that were stored in lower case, and could be two different ones, such as `mW` and `MW`."""
     lower = {feature.unit for feature in certificate.inputs.encoding if feature.unit and not feature.exact_unit}
     return sorted(filter(_DEPENDS_ON_CASE.search, lower))
 
 
-def _labels_refused_rows(certificate: Certificate, gate: str) -> bool:
+def labels_refused_rows(certificate: Certificate, gate: str) -> bool:
     """Whether the standalone file gives a refused row a real class. `gate` is the environment that wrote the file."""
     has_file = bool(certificate.standalone and certificate.standalone.file)
     has_integer_labels = any(isinstance(label, int) for label in certificate.classes)
