@@ -78,9 +78,7 @@ class Observation:
             with suppress(ValueError):  # its process was killed
                 noted = json.loads(file.read_bytes())
                 found.models.update(map(Path, noted["models"]))
-                found.transformers.update(
-                    map(Path, noted.get("transformers", ()))
-                )  # a stored observer may omit them
+                found.transformers.update(map(Path, noted.get("transformers", ())))  # a stored observer may omit them
                 for warning in noted["warnings"]:
                     notices.warn(warning)
         return found
