@@ -1,6 +1,7 @@
 """The tutorial of deliveries, with an origin whose records are on four validators."""
 
 import json
+import time
 from dataclasses import replace
 
 from harness.documentation.sites import follow_tutorial
@@ -27,6 +28,9 @@ def test_a_model_that_validators_vouch_for_is_served_at_another_site_until_its_r
     with Machine(tmp_path).running() as lab:
         use_validators(lab, anchoring, tmp_path / "writer.key")
         verified, shown = follow_tutorial(lab)
+        for folder in ("first", "second"):  # the proofs have different blocks with the same state
+            time.sleep(3)
+            lab.polyshare("fetch", "local/penguins", "-o", folder)
     assert verified.startswith("VERIFIED\n")
     for report in (verified, shown):
         assert "of 4 validators" in report

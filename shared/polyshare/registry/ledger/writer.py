@@ -165,7 +165,8 @@ class ChainLedger:
         now = int(time.time())  # before the block is read, so that no later block is older
         proof = self._prover.prove(address, since, move)
         if self._log is not None:
-            proof.block.header = self._log.header_for(proof.block.header)
+            if not proof.block.keys:  # the keys of validators' seals fit only their own header
+                proof.block.header = self._log.header_for(proof.block.header)
             proof.log = self._log.prove(proof.block.header, logged, newest_at=now)
         return proof
 
