@@ -94,9 +94,9 @@ TOURS = {
         ("alias retrain local/species@next --stop", "next"),
         ("alias unrequire local/species@next", "ALIAS"),
         ("alias remove local/species@next", "next"),
-        ('revoke local/digits@2 --reason "wrong labels"', "revoked"),
+        ('revoke local/digits@2 --reason "wrong labels" --same-files this', "revoked"),
         ("prune local/digits --keep 1 --dry-run", "keep: among the newest"),
-        ("erase local/digits@1 --yes {digits}", "erased"),
+        ("erase local/digits@1 --yes {digits} --same-files all", "erased"),
     ],
     "ledger": [
         ("ledger key --key-file owner.key", "0x"),
