@@ -81,7 +81,7 @@ def test_network_that_computes_with_a_table_is_refused(trainings, tmp_path, hold
 def kinds_found(folder, data, model):
     write(folder / "data/train", data)
     write(folder / "model", model)
-    return {finding.kind for finding in search(folder / "model", folder / "data", None, {})}
+    return {finding.kind for finding in search(folder / "model", folder / "data", None, {}, {})}
 
 
 def judge_tables(folder, pairs):
