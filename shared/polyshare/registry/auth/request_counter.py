@@ -1,23 +1,32 @@
-"""Counts requests in this process's memory, with the library `limits`."""
+"""Counts requests in this process's memory.
+
+The library `limits` would start a thread every 10 ms to expire its counters, which took a tenth of a read's time.
+"""
 
 from __future__ import annotations
 
 import math
+import threading
 import time
-from functools import cached_property
-from typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from limits.strategies import RateLimiter
+from collections.abc import Hashable
+from dataclasses import dataclass
 
 WINDOW_SECONDS = 10  # short, because clients give up after a minute
 
 
-class RequestCounter:
-    """Counts requests in fixed windows of time.
+@dataclass(slots=True)
+class _Window:
+    end: float
+    count: int = 0
 
-    `limits` is imported with the first counted request, because functions that only get events never need it.
-    """
+
+class RequestCounter:
+    """Counts requests in fixed windows of time. A window begins with its first request."""
+
+    def __init__(self) -> None:
+        self._windows: dict[Hashable, _Window] = {}
+        self._next_cleaning = 0.0
+        self._lock = threading.Lock()
 
     def count(self, key: str, most: int, alike: str = "", seconds: int = WINDOW_SECONDS) -> int:
         """Count a request for `key`. Returns 0 if the request is allowed, and otherwise the seconds to wait.
@@ -25,21 +34,24 @@ class RequestCounter:
         The first `most` requests in each window of `seconds` are allowed. `alike` identifies equivalent requests: after
         one of them was allowed, the others are allowed for one window without being counted.
         """
-        from limits import RateLimitItemPerSecond
-
-        limit, once = RateLimitItemPerSecond(most, seconds), RateLimitItemPerSecond(1, seconds)
-        if alike and not self._limiter.test(once, key, alike):
-            return 0
-        if self._limiter.hit(limit, key):
+        now = time.monotonic()
+        with self._lock:
+            self._forget_ended(now)
+            if alike and self._open((key, alike), now):
+                return 0
+            window = self._windows[key] = self._open(key, now) or _Window(now + seconds)
+            window.count += 1
+            if window.count > most:
+                return math.ceil(window.end - now)
             if alike:
-                self._limiter.hit(once, key, alike)
+                self._windows[key, alike] = _Window(now + seconds)
             return 0
-        remaining = self._limiter.get_window_stats(limit, key).reset_time - time.time()
-        return max(1, math.ceil(remaining))
 
-    @cached_property
-    def _limiter(self) -> RateLimiter:
-        from limits.storage import MemoryStorage
-        from limits.strategies import FixedWindowRateLimiter
+    def _open(self, key: Hashable, now: float) -> _Window | None:
+        window = self._windows.get(key)
+        return window if window and window.end > now else None
 
-        return FixedWindowRateLimiter(MemoryStorage())
+    def _forget_ended(self, now: float) -> None:
+        if now >= self._next_cleaning:
+            self._windows = {key: window for key, window in self._windows.items() if window.end > now}
+            self._next_cleaning = now + WINDOW_SECONDS
