@@ -11,7 +11,7 @@ import os
 import re
 import shutil
 import signal
-import sqlite3  # noqa: F401  # first: conda-forge's needs a newer libstdc++ than the one that some wheels would load
+import sqlite3  # noqa: F401  # before any wheel loads the system's libstdc++, which is too old for conda-forge's SQLite
 import sys
 from collections.abc import Iterator
 from pathlib import Path

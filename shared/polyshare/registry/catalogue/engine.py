@@ -197,8 +197,9 @@ def _begin_postgresql(connection: PoolProxiedConnection, writes: bool | None, fl
     assert driver is not None
     if driver.autocommit:
         return
-    # BEGIN READ WRITE would override a read-only server.
-    statements = ["BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY" if writes is False else "BEGIN"]
+    is_reading = writes is False
+    # A write begins with a plain BEGIN, because BEGIN READ WRITE would override a read-only server.
+    statements = ["BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY" if is_reading else "BEGIN"]
     statements += connection.info.get(_LOCAL_LIMITS, ())
     if writes and not flushed:
         statements.append("SET LOCAL synchronous_commit = off")

@@ -54,6 +54,7 @@ Files = Mapping[str, sa.Row[Any]]  # by path
 
 
 def inferred_findings(ports: Ports, model: Asset, translations: Sequence[Asset]) -> Iterator[RowValueFinding]:
+    """The findings about a trained model and its translations. This reads the store, so the caller holds no lock."""
     revision = model.training_request.get("contract") if model.training_request else None
     with ports.catalogue.reading() as connection:
         files = {row.path: row for row in file_rows(connection, model.id, ["result"])}
